@@ -27,9 +27,9 @@ type Broker struct {
 	Out         Rate      `json:"outPerSecond,omitempty" col:"OUT,drop=3"`
 	Started     time.Time `json:"started,omitzero"`
 	Dirs        string    `json:"failedLogDirs,omitempty" col:"FAILED DIRS,bad,drop=5"`
-	Silent      bool      `json:"silent,omitempty" col:"SILENT,bad,drop=5"` // it is registered, but did not answer
-	Leaving     Stage     `json:"leaving,omitempty" col:"LEAVING,bad"`      // only set for people to see
-	Denied      bool      `json:"-"`                                        // the user may not read its status
+	Silent      bool      `json:"silent,omitempty" col:"SILENT,bad,drop=5"`   // it is registered, but did not answer
+	Leaving     Stage     `json:"leaving,omitempty" col:"LEAVING,bad,drop=5"` // only set for people to see
+	Denied      bool      `json:"-"`                                          // the user may not read its status
 	// Throttle is the rate in bytes a second to which the broker limits throttled replicas; 0 if there are none.
 	Throttle Bytes    `json:"throttle,omitempty"`
 	Limits   []Limit  `json:"limits,omitempty"`  // that are near or reached

@@ -185,6 +185,7 @@ type column struct {
 	cells   []string
 	command bool // its values are commands to paste
 	bad     bool // any value in it is a problem
+	address bool // of a broker, so the value down is a problem
 	drop    int  // order in which columns are left out on a narrow terminal, 1 first; 0 for never
 }
 
@@ -239,7 +240,7 @@ func tableOf(rows any, wide bool) table {
 		if !ok || tag.wide && !wide {
 			continue
 		}
-		c := column{head: tag.head, drop: tag.drop, bad: tag.bad, command: tag.command}
+		c := column{head: tag.head, drop: tag.drop, bad: tag.bad, command: tag.command, address: tag.head == "ADDRESS"}
 		filled := false
 		for i := range v.Len() {
 			text := cell(v.Index(i).FieldByIndex(f.Index))
@@ -399,7 +400,7 @@ func (t *table) write(w io.Writer, width int) {
 func (t *table) writeRow(w io.Writer, cells []string, widths []int, colour bool) {
 	var line strings.Builder
 	for i, c := range cells {
-		if colour && (t.columns[i].bad && c != "-" || c == down && t.columns[i].head == "ADDRESS") {
+		if colour && (t.columns[i].bad && c != "-" || t.columns[i].address && c == down) {
 			line.WriteString(amber + c + plain)
 		} else {
 			line.WriteString(c)
