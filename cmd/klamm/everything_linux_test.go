@@ -83,7 +83,7 @@ func TestEverythingSwitchedOn(t *testing.T) {
 	t.Run("console", func(t *testing.T) {
 		browser := testcluster.NewBrowser(t, cluster.Web, nil)
 		browser.SignIn("admin", "secret")
-		browser.VisitEveryKindOfPage()
+		browser.VisitEveryKindOfPage("and 2 would be left") // no broker can give up its replicas
 	})
 }
 

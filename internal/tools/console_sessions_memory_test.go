@@ -22,7 +22,9 @@ import (
 // signedIn returns a browser with a new session of the user mira.
 func newSession(t *testing.T, r *testbroker.Broker) *http.Client {
 	jar, _ := cookiejar.New(nil)
-	browser := &http.Client{Jar: jar}
+	// A shared pool would close and open connections, and the broker's limit counts those until it sees their end.
+	browser := &http.Client{Jar: jar, Transport: &http.Transport{MaxConnsPerHost: 1}}
+	t.Cleanup(browser.CloseIdleConnections)
 	resp, err := browser.PostForm(r.Web+"/login", url.Values{"user": {"mira"}, "password": {"m"}, "to": {"/audit"}})
 	if err != nil {
 		t.Fatal(err)
