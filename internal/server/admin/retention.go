@@ -77,7 +77,7 @@ func reasonOfHold(e retention.Effect) klammapi.RetentionReason {
 }
 
 // recordTime returns a time that derives from the timestamp of a record, or the zero time if it is unknown or beyond
-// the year 9999. A producer that sends microseconds gets there, and such a time would fail the JSON of a whole response.
+// the year 9999. A producer that sends microseconds gets there, and JSON would refuse the whole response for it.
 func recordTime(ms int64) time.Time {
 	if at := time.UnixMilli(ms).UTC(); ms > 0 && at.Year() <= 9999 {
 		return at
