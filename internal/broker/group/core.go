@@ -160,6 +160,8 @@ func (c *Core) handle(ev Event) {
 		c.removePartitions(e)
 	case TopicsReplaced:
 		c.removeReplaced(e)
+	case DeletionsFound:
+		c.resetMissed(e)
 	case ResetPositions:
 		c.handleReset(e)
 	case Withhold:
@@ -205,7 +207,7 @@ func (c *Core) stepLoading(ev Event) {
 		c.unload()
 	case Request:
 		c.reply(tokenOf(e), whileLoading(e))
-	case ExpireOffsets, TimerFired, Appended, TopicsReplaced, OffsetsSaved:
+	case ExpireOffsets, TimerFired, Appended, TopicsReplaced, DeletionsFound, OffsetsSaved:
 		// There is no state yet. Offsets expire in the next round.
 	}
 }

@@ -123,6 +123,37 @@ func (e TopicsReplaced) outdates(topic string, o offset) bool {
 	return !present.IsZero() && present != o.topicID
 }
 
+// HasMembers reports whether any group has members. It may be called during a load.
+func (c *Core) HasMembers() bool {
+	for _, g := range c.groups {
+		if g.Status().Members > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// resetMissed begins the resets of deletions that the log lacks, for the groups without offsets in those topics. The
+// other groups get theirs when their offsets are removed. A member that has read but not yet committed would otherwise
+// commit its position into the next topic of the name, and the group would skip the records before it.
+func (c *Core) resetMissed(e DeletionsFound) {
+	for _, topic := range sortedKeys(e.Topics) {
+		d := e.Topics[topic]
+		if present, _ := c.topics.ByName(topic); present.ID == d.ID {
+			continue // PartitionsDeleted is still to arrive
+		}
+		isAfter := func(r *reset) bool {
+			return r.deleted == d.ID || r.until == 0 || r.until-drainMs+c.shift >= Time(d.AtMs)
+		}
+		for _, id := range sortedKeys(c.groups) {
+			g := c.groups[id]
+			if g.isReading(topic) && !g.hasOffsetsIn(topic) && !slices.ContainsFunc(g.resetsIn(topic), isAfter) {
+				g.resetDeleted(map[string]cluster.TopicID{topic: d.ID}, nil)
+			}
+		}
+	}
+}
+
 // removeOffsets removes the selected offsets of each group and writes their tombstones. topicIDs are for offsets
 // without one. A group that is left with nothing stays until the next round of expiry, as in Kafka 4, because scripts
 // delete groups after their topics.

@@ -181,6 +181,12 @@ type (
 		Deleted map[string]Time
 	}
 
+	// DeletionsFound reports recent deletions, by the names of their topics. The former coordinator may have missed
+	// them, or its records about them may be lost. It follows TopicsReplaced.
+	DeletionsFound struct {
+		Topics map[string]cluster.TopicDeletion
+	}
+
 	// OffsetsSaved reports that the offsets of one OffsetsDropped are saved, or that nobody needs them.
 	OffsetsSaved struct{ TopicID cluster.TopicID }
 
@@ -283,6 +289,7 @@ func (DeleteOffsets) event()     {}
 func (CollectStats) event()      {}
 func (PartitionsDeleted) event() {}
 func (TopicsReplaced) event()    {}
+func (DeletionsFound) event()    {}
 func (OffsetsSaved) event()      {}
 func (ExpireOffsets) event()     {}
 func (TimerFired) event()        {}

@@ -87,6 +87,15 @@ func TestPredecessorsAreDeletedTopicsWhoseNamesAreInUse(t *testing.T) {
 	if got, err := p.Replaced(t.Context(), asked); err != nil || !maps.Equal(got, map[string]int64{"again": 30}) {
 		t.Errorf("got %v, %v", got, err)
 	}
+	want := map[string]cluster.TopicDeletion{"again": {ID: cluster.TopicID{1, 1}, AtMs: 30},
+		"gone": {ID: cluster.TopicID{1, 3}, AtMs: 40}, "going": {ID: cluster.TopicID{1, 5}, AtMs: 60},
+		"unasked": {ID: cluster.TopicID{1, 6}, AtMs: 70}}
+	if got, err := p.DeletedSince(t.Context(), 15); err != nil || !maps.Equal(got, want) {
+		t.Errorf("deleted since 15: %v, %v", got, err)
+	}
+	if got, err := p.DeletedSince(t.Context(), 71); err != nil || len(got) > 0 {
+		t.Errorf("deleted since 71: %v, %v", got, err)
+	}
 	fates, err := p.Fates(t.Context(), commitsFor(cluster.TopicID{9}, 0, "again", "gone"))
 	if err != nil || !maps.Equal(fates.IDs, map[string]cluster.TopicID{"again": {2}}) {
 		t.Errorf("ids: %v, %v", fates.IDs, err)

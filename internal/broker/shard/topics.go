@@ -22,6 +22,8 @@ type Topics interface {
 	// Replaced returns those of the sorted topics that had a predecessor of the same name, with the time of its
 	// deletion in milliseconds since 1970.
 	Replaced(ctx context.Context, topics []string) (map[string]int64, error)
+	// DeletedSince returns the last deletion of each name that is in the trash, unless it was before a time of day.
+	DeletedSince(ctx context.Context, ms int64) (map[string]cluster.TopicDeletion, error)
 	// Purged returns those of the topics that neither exist nor are in the trash.
 	Purged(ctx context.Context, ids []cluster.TopicID) ([]cluster.TopicID, error)
 }

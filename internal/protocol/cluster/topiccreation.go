@@ -9,6 +9,12 @@ type TopicCreation struct {
 	Partitions int32 // their present number; 0 if it is unknown
 }
 
+// TopicDeletion describes a deleted topic.
+type TopicDeletion struct {
+	ID   TopicID
+	AtMs int64 // time of day
+}
+
 // TopicCommits describes the offsets that groups have committed under a topic's name.
 type TopicCommits struct {
 	IDs    []TopicID // of their topics, each once; zero for offsets without one

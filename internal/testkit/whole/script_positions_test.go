@@ -238,3 +238,37 @@ func TestATransactionalProducerCommitsAgainWhenItsConsumerHasFetchedTheOffset(t 
 		want(6)
 	})
 }
+
+// The group has no offset that would tell the next coordinator of the deletion.
+func TestAMemberSkipsNothingIfItsCoordinatorDiesWithTheResetOfADeletion(t *testing.T) {
+	simulate(t, with("four-brokers"), func(w *world) {
+		orders := w.newTopic("orders")
+		old := orders.produce(20)
+		orders.startMember(kafkaPython)
+		orders.awaitRead(old)
+		var reconnects []func()
+		for _, m := range w.brokers() {
+			reconnects = append(reconnects, m.cutLinks(memberHost))
+		}
+		var coordinator *machine
+		w.request("find the coordinator", func(ctx context.Context, client *kgo.Client) error {
+			group := orders.group(keepingGroup)
+			found := kadm.NewClient(client).FindGroupCoordinators(ctx, group)[group]
+			if found.Err == nil {
+				coordinator = w.broker(found.NodeID)
+			}
+			return found.Err
+		})
+		repair := coordinator.cutLinks(coordinator.peers()...)
+		w.together(orders.delete, func() {
+			w.sleep(5 * time.Second) // the deletion first waits for its leaders
+			coordinator.kill()
+			repair()
+		})
+		orders.createAgain()
+		coordinator.start() // an earlier start would repeat the news of the deletion
+		orders.produce(100)
+		w.together(reconnects...)
+		orders.awaitGroup(keepingGroup, time.Now())
+	})
+}

@@ -31,8 +31,9 @@ type groups struct {
 	reported group.Size
 	client   string // of the request in work; "" for other events
 
-	loaded bool
-	ended  []group.TxnEnded // markers that were appended during the load
+	loaded       bool
+	ended        []group.TxnEnded // markers that were appended during the load
+	lastRecordMs int64            // timestamp of the last record that was loaded
 
 	held                 []heldRequest // in the order of their arrival
 	heldCommits          map[committer]bool

@@ -346,6 +346,10 @@ func (s storedTopics) Fates(_ context.Context, topics map[string]cluster.TopicCo
 	return f, err
 }
 
+func (storedTopics) DeletedSince(context.Context, int64) (map[string]cluster.TopicDeletion, error) {
+	return nil, nil
+}
+
 func (s storedTopics) Replaced(context.Context, []string) (map[string]int64, error) {
 	return s.b.replaced, nil
 }

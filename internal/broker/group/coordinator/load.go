@@ -14,13 +14,16 @@ import (
 )
 
 // Reset implements shard.Machine. The next attempt finds the markers so far in the log.
-func (s *groups) Reset() { s.core, s.ended = s.core.Again(), nil }
+func (s *groups) Reset() { s.core, s.ended, s.lastRecordMs = s.core.Again(), nil, 0 }
 
 // FinishLoad implements shard.Machine. It removes the offsets of topics that were deleted while no broker coordinated
-// these groups.
+// these groups, and resets the positions in them.
 func (s *groups) FinishLoad(ctx context.Context, run func(func()) error) error {
 	var committed []group.CommittedPartition
-	if err := run(func() { committed = s.core.Committed() }); err != nil {
+	var hasMembers bool
+	var lastRecordMs int64
+	err := run(func() { committed, hasMembers, lastRecordMs = s.core.Committed(), s.core.HasMembers(), s.lastRecordMs })
+	if err != nil {
 		return err
 	}
 	gone, ids, err := s.deletedUnseen(ctx, committed)
@@ -28,6 +31,10 @@ func (s *groups) FinishLoad(ctx context.Context, run func(func()) error) error {
 		return err
 	}
 	replaced := s.replacedUnseen(ctx, committed)
+	var recent map[string]cluster.TopicDeletion
+	if hasMembers {
+		recent = s.deletedAfter(ctx, lastRecordMs)
+	}
 	return run(func() {
 		for _, e := range s.ended {
 			s.step(e)
@@ -39,6 +46,7 @@ func (s *groups) FinishLoad(ctx context.Context, run func(func()) error) error {
 		if len(ids)+len(replaced) > 0 {
 			s.step(group.TopicsReplaced{IDs: ids, Deleted: replaced})
 		}
+		s.step(group.DeletionsFound{Topics: recent})
 	})
 }
 
@@ -142,6 +150,19 @@ func (s *groups) replacedUnseen(ctx context.Context, committed []group.Committed
 	return out
 }
 
+// deletedAfter returns the deletions that may have come after the last record of the log. A coordinator has seen the
+// earlier ones, and members that have joined since then must not lose their positions.
+func (s *groups) deletedAfter(ctx context.Context, lastRecordMs int64) map[string]cluster.TopicDeletion {
+	ctx, cancel := context.WithTimeout(ctx, topicsGoneTimeout)
+	defer cancel()
+	deleted, err := s.c.o.Topics.DeletedSince(ctx, lastRecordMs-clockSkew.Milliseconds())
+	if err != nil {
+		s.Log().Warn("cannot read from the metadata store which topics were just deleted; consumers may keep their "+
+			"positions in the next topics with those names", "err", err)
+	}
+	return deleted
+}
+
 // topicsGoneTimeout limits the wait for the metadata store during a load, because the load can end without it.
 const topicsGoneTimeout = 2 * time.Second
 
@@ -154,6 +175,7 @@ func (s *groups) Load(b record.Batch, from int64) error {
 	for _, ev := range events {
 		if r, ok := ev.(group.LoadRecord); ok {
 			s.c.noteKey(r.Key)
+			s.lastRecordMs = b.MaxTimestamp
 		}
 		s.step(ev)
 	}

@@ -229,6 +229,34 @@ func TestATransactionWithOffsetsOfAnAutoCreatedTopicMustAbort(t *testing.T) {
 	s.wantCode("commit", s.commit("a", 2, 0, &group.Producer{ID: 1}), cluster.IllegalGeneration)
 }
 
+func TestADeletionThatTheLogLacksOnlyResetsAGroupWithoutOffsets(t *testing.T) {
+	for _, hasCommitted := range []bool{false, true} {
+		s := newStory(t)
+		s.send(s.joining("a"))
+		if hasCommitted {
+			s.commit("a", 2, 0, nil)
+		}
+		s.Load(s.log)
+		records := len(s.log)
+		present, _ := s.View.ByName("t")
+		s.Step(group.DeletionsFound{Topics: map[string]cluster.TopicDeletion{"t": {ID: present.ID}}})
+		if len(s.log) > records {
+			t.Errorf("a deletion that is still to arrive has begun a reset: %v", s.log[records:])
+		}
+		found := group.DeletionsFound{Topics: map[string]cluster.TopicDeletion{"t": {ID: cluster.TopicID{0xff}}}}
+		s.Step(found)
+		s.Step(found)
+		wantResets, wantCode := 1, cluster.IllegalGeneration
+		if hasCommitted {
+			wantResets, wantCode = 0, cluster.None
+		}
+		if got := len(s.log) - records; got != wantResets {
+			t.Errorf("%d resets, want %d", got, wantResets)
+		}
+		s.wantCode("the old position", s.commit("a", 2, 1, &group.Producer{ID: 1}), wantCode)
+	}
+}
+
 func TestAResetTakesTheActiveTaskOfItsPartition(t *testing.T) {
 	s := newStory(t)
 	s.send(s.joining("a"))
