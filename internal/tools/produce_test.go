@@ -7,13 +7,16 @@ import (
 	"fmt"
 	"hash/crc32"
 	"math/rand/v2"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
+	"github.com/twmb/franz-go/pkg/sr/srfake"
 
 	"klamm/internal/klammapi"
 	"klamm/internal/testkit/schemagen"
@@ -284,6 +287,43 @@ func TestAKeyFindsItsPartition(t *testing.T) {
 	u.run(`produce split --key '{"id": 8, "r": "eu"}' --tombstone`, 0)
 	u.run(`produce split --key '{"r": "eu", "id": 9}' d`, 0)
 	u.wantSame(s.live("split"), []string{`1 {"id":9,"r":"eu"}`})
+}
+
+func TestAKeyKeepsItsSchemaIfTheRegistryIsSlow(t *testing.T) {
+	t.Parallel()
+	registry := srfake.New()
+	t.Cleanup(registry.Close)
+	const key = `{"type":"record","name":"K","doc":"%d","fields":[{"name":"id","type":"int"}]}`
+	for n := 1; n <= 2; n++ {
+		registry.SeedSchema("t-key", n, n, sr.Schema{Schema: fmt.Sprintf(key, n)})
+	}
+	var stalls atomic.Int32
+	var isBusy atomic.Bool
+	registry.Intercept(func(w http.ResponseWriter, r *http.Request) bool {
+		switch {
+		case r.URL.Path != "/schemas/ids/1":
+			return false
+		case isBusy.Load():
+			http.Error(w, `{"error_code":503,"message":"busy"}`, http.StatusServiceUnavailable)
+		case stalls.Add(-1) >= 0:
+			<-r.Context().Done()
+		default:
+			return false
+		}
+		return true
+	})
+	b, u := startWithRegistry(t)
+	const stored = "\x00\x00\x00\x00\x01\x0e"
+	u.run("topic create t -p 1 cleanup.policy=compact", 0)
+	writeRecords(t, b, "t", &kgo.Record{Key: []byte(stored), Value: []byte("old")})
+	produce := `produce t --key '{"id":7}' new --registry ` + registry.URL()
+	stalls.Store(1)
+	u.run(produce, 0)
+	stalls.Store(100)
+	u.run(produce+" --timeout 1s", 6, "could not read the newest records of t")
+	isBusy.Store(true)
+	u.run(produce, 1, "could not read the schema of the newest keys of t")
+	u.wantSame(storedIn(t, b).live("t"), []string{"0 " + stored})
 }
 
 func TestAKeyFindsItsBytes(t *testing.T) {

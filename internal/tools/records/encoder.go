@@ -131,6 +131,10 @@ func newPartEncoder(ctx context.Context, r ComposeRequest, part schemas.Part, ch
 		e.findsByName = !isOff && s.isEmpty && part == schemas.ValuePart
 		return e, nil
 	}
+	if err := e.sample.failure; err != nil {
+		return nil, &ops.Error{Cause: err, Next: "Try again.",
+			Text: fmt.Sprintf("could not read the schema of the newest %ss of %s: %v", part, e.topic, err)}
+	}
 	err = e.addSampled(ctx)
 	e.findsByName = err == nil && e.usual.Format != schemas.JSON // its documents may have any member
 	return e, err

@@ -30,6 +30,7 @@ type sample struct {
 	topic     kadm.TopicDetail
 	isEmpty   bool // the topic is known to have no records
 	isMissing bool // it has some that the user may read, but their leaders have not sent any
+	isLate    bool // the time has ended before any record came, or before their schemas did
 
 	records, bytes int
 	keys           []placedKey // each once
@@ -49,6 +50,7 @@ type sampledPart struct {
 	// unknown counts those that begin like a record with a schema, but cannot be decoded. unknownID is the id in one.
 	unknown   int
 	unknownID string
+	failure   error // of a registry that could not say which schema one of them has
 }
 
 // sampledType is a type of a schema that records have.
@@ -59,12 +61,17 @@ type sampledType struct {
 	newest   time.Time
 }
 
-// takeSample reads the sample of a topic. r has its name, and may have a Fetcher. registry may be nil. The work goes on
-// without a sample if the brokers do not answer in time.
-func takeSample(ctx context.Context, c *ops.Client, r Read, topic kadm.TopicDetail, registry *ops.Registry) *sample {
-	s := &sample{topic: topic, parts: map[schemas.Part]*sampledPart{schemas.KeyPart: {}, schemas.ValuePart: {}}}
-	ctx, cancel := context.WithTimeout(ctx, optionalTimeout)
+// takeSample reads the sample of a topic, for a limited time. r has its name, and may have a Fetcher. registry may be
+// nil.
+func takeSample(ctx context.Context, c *ops.Client, r Read, topic kadm.TopicDetail, registry *ops.Registry,
+	limit time.Duration) *sample {
+	key, value := &sampledPart{}, &sampledPart{}
+	s := &sample{topic: topic, parts: map[schemas.Part]*sampledPart{schemas.KeyPart: key, schemas.ValuePart: value}}
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+	defer func() {
+		s.isLate = ctx.Err() != nil && mayRead(topic) && (s.records == 0 || key.unknown+value.unknown > 0)
+	}()
 	isComplete := true
 	r.Partition, r.Offset, r.Skipped = -1, -1, func(int32) { isComplete = false }
 	from, until, err := offsetsFor(ctx, c, r, topic, nil)
@@ -98,7 +105,10 @@ func (s *sample) add(ctx context.Context, rec *kgo.Record, registry *ops.Registr
 	}
 	for part, counts := range s.parts {
 		if f := part.Of(rec); f.Data() != nil {
-			d, _ := decodeBriefly(ctx, registry, f, meter) // then it has no Schema
+			d, err := decodeBriefly(ctx, registry, f, meter) // then it has no Schema
+			if schemas.IsUnavailable(err) {
+				counts.failure = err
+			}
 			counts.add(f, d, rec.Timestamp)
 		}
 	}

@@ -68,7 +68,7 @@ func (r *Registry) decodeUnasked(ctx context.Context, f Field, ref reference, da
 	_, lacksMemory := err.(noMemory)
 	switch {
 	// The registry only denies an id that it has.
-	case err == nil, expected, f.header != nil, lacksMemory, isUnavailable(err), statusOf(err) == http.StatusForbidden:
+	case err == nil, expected, f.header != nil, lacksMemory, IsUnavailable(err), statusOf(err) == http.StatusForbidden:
 		return decoded, err
 	case statusOf(err) == http.StatusNotFound, errors.Is(err, errFlooded):
 		return stored, nil

@@ -195,13 +195,13 @@ func (r *Registry) noteFailure(id reference, err error) {
 	}
 	r.failed[id] = err
 	r.failures[r.flooder(id)]++
-	if isUnavailable(err) {
+	if IsUnavailable(err) {
 		r.paused = err
 	}
 }
 
-// isUnavailable reports whether other requests would fail in the same way.
-func isUnavailable(err error) bool {
+// IsUnavailable reports whether other requests would fail in the same way.
+func IsUnavailable(err error) bool {
 	_, unreachable := errors.AsType[*url.Error](err)
 	return unreachable || statusOf(err) == http.StatusServiceUnavailable
 }
