@@ -3,11 +3,13 @@ package tools_test
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -198,6 +200,34 @@ func TestACopyRefusesWhatTheConsumersOfItsTargetCannotRead(t *testing.T) {
 	u.run("topic copy dead empty --yes --mix-formats --max-messages 1 --filter 'totl != 5'", 2, "Did you mean total?", "selects every record")
 	u.wantSame(u.records("orders", "%s"), nil)
 	u.run("topic copy dead orders --yes --filter 'total > 0'", 0, "Copied 1 record")
+}
+
+func TestACopyKnowsTheSchemasOfItsTargetIfTheRegistryIsSlow(t *testing.T) {
+	t.Parallel()
+	registry := srfake.New()
+	t.Cleanup(registry.Close)
+	for i, name := range []string{"Order", "Refund"} {
+		schema := fmt.Sprintf(`{"type":"record","name":"%s","fields":[{"name":"id","type":"int"}]}`, name)
+		registry.SeedSchema(name, 1, i+1, sr.Schema{Schema: schema})
+	}
+	var stalls atomic.Int32
+	registry.Intercept(func(_ http.ResponseWriter, r *http.Request) bool {
+		if r.URL.Path != "/schemas/ids/2" || stalls.Add(-1) < 0 {
+			return false
+		}
+		<-r.Context().Done()
+		return true
+	})
+	b, u := startWithRegistry(t)
+	for i, topic := range []string{"orders", "refunds"} {
+		u.run("topic create "+topic+" -p 1", 0)
+		writeRecords(t, b, topic, &kgo.Record{Value: []byte{0, 0, 0, 0, byte(i + 1), 14}})
+	}
+	command := "topic copy orders refunds --yes --registry " + registry.URL()
+	stalls.Store(100)
+	u.run(command+" --timeout 1s", 6, "could not read the newest records of refunds")
+	stalls.Store(1)
+	u.run(command, 0, "Copied 1 record")
 }
 
 func TestARefusedRecordEndsACopyAndTheRestCanBeCopied(t *testing.T) {

@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"klamm/internal/base/shell"
 	"klamm/internal/tools/ops"
 	"klamm/internal/tools/schemas"
 )
@@ -57,7 +56,7 @@ func NewComposer(ctx, lookup context.Context, client *ops.Client, r ComposeReque
 	}
 	s := &sample{}
 	if r.Registry != nil {
-		if err := c.awaitSample(lookup); err != nil {
+		if c.sample, err = awaitSample(lookup, client, r.Read, c.topic, r.Registry); err != nil {
 			return c, err
 		}
 		s = c.sample
@@ -66,20 +65,6 @@ func NewComposer(ctx, lookup context.Context, client *ops.Client, r ComposeReque
 		c.key, err = newPartEncoder(lookup, r, schemas.KeyPart, r.Key, s)
 	}
 	return c, err
-}
-
-// awaitSample takes the sample, again and for longer while it is late. Without it, a key could get another schema id
-// than it has in the topic, and so be another key, and a value could get the wrong type. The first limit is short, so
-// that one silent leader does not hold up a sample of the other partitions.
-func (c *Composer) awaitSample(ctx context.Context) error {
-	for limit := optionalTimeout; ctx.Err() == nil; limit *= 2 {
-		if c.sample = takeSample(ctx, c.client, c.Read, c.topic, c.Registry, limit); !c.sample.isLate {
-			return nil
-		}
-	}
-	return &ops.Error{Kind: ops.TimedOut, Cause: ctx.Err(),
-		Text: fmt.Sprintf("could not read the newest records of %s and their schemas in time", c.Read.Topic),
-		Next: "Try again, or see the leaders: " + shell.Command("klamm partition list", c.Read.Topic)}
 }
 
 func (c *Composer) sampled(ctx context.Context) *sample {

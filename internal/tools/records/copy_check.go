@@ -41,7 +41,12 @@ func (cp *Copy) examineTarget(ctx context.Context, c *ops.Client) error {
 				klammapi.Plural(targets, "partition")), Next: "Leave it out, so that the keys choose the partitions."}
 		}
 	}
-	s := takeSample(ctx, c, Read{Topic: cp.To}, cp.target.leaders.topic, cp.Registry, optionalTimeout)
+	lookup, cancel := context.WithTimeout(ctx, cp.Timeout)
+	defer cancel()
+	s, err := awaitSample(lookup, c, Read{Topic: cp.To}, cp.target.leaders.topic, cp.Registry)
+	if err != nil {
+		return err
+	}
 	cp.check.sample = s
 	isItself := cp.To == cp.Read.Topic
 	cp.check.isCompacted = strings.Contains(cp.target.leaders.settings["cleanup.policy"], "compact")

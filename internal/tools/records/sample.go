@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"math"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/tools/ops"
 	"klamm/internal/tools/schemas"
 )
@@ -59,6 +61,24 @@ type sampledType struct {
 	name     string
 	inHeader bool
 	newest   time.Time
+}
+
+// awaitSample takes the sample, again and for longer while it is late. Without it, a key could get another partition or
+// schema id than it has in the topic, and so be another key, and a value could get the wrong type. The first limit is
+// short, so that one silent leader does not hold up a sample of the other partitions.
+func awaitSample(ctx context.Context, c *ops.Client, r Read, topic kadm.TopicDetail,
+	registry *ops.Registry) (*sample, error) {
+	for limit := optionalTimeout; ; limit *= 2 {
+		s := takeSample(ctx, c, r, topic, registry, limit)
+		if !s.isLate {
+			return s, nil
+		}
+		if ctx.Err() != nil {
+			return s, &ops.Error{Kind: ops.TimedOut, Cause: ctx.Err(),
+				Text: fmt.Sprintf("could not read the newest records of %s and their schemas in time", r.Topic),
+				Next: "Try again, or see the leaders: " + shell.Command("klamm partition list", r.Topic)}
+		}
+	}
 }
 
 // takeSample reads the sample of a topic, for a limited time. r has its name, and may have a Fetcher. registry may be
