@@ -137,6 +137,7 @@ func (c *Core) HasMembers() bool {
 // other groups get theirs when their offsets are removed. A member that has read but not yet committed would otherwise
 // commit its position into the next topic of the name, and the group would skip the records before it.
 func (c *Core) resetMissed(e DeletionsFound) {
+	groups := sortedKeys(c.groups)
 	for _, topic := range sortedKeys(e.Topics) {
 		d := e.Topics[topic]
 		if present, _ := c.topics.ByName(topic); present.ID == d.ID {
@@ -145,7 +146,7 @@ func (c *Core) resetMissed(e DeletionsFound) {
 		isAfter := func(r *reset) bool {
 			return r.deleted == d.ID || r.until == 0 || r.until-drainMs+c.shift >= Time(d.AtMs)
 		}
-		for _, id := range sortedKeys(c.groups) {
+		for _, id := range groups {
 			g := c.groups[id]
 			if g.isReading(topic) && !g.hasOffsetsIn(topic) && !slices.ContainsFunc(g.resetsIn(topic), isAfter) {
 				g.resetDeleted(map[string]cluster.TopicID{topic: d.ID}, nil)

@@ -150,12 +150,18 @@ func (t *Topics) Creations(ctx context.Context, topics []string) (map[string]clu
 	return out, nil
 }
 
+// readTrash returns the topics in the trash, also the restored ones.
+func (t *Topics) readTrash(ctx context.Context) ([]coord.TrashNode, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	deleted, _, err := t.trash.Read(ctx, t.Store)
+	return deleted, err
+}
+
 // DeletedSince returns the last deletion of each name, unless it was before a time of day. It only knows the topics in
 // the trash, and leaves out those that a restore has brought back, displaced or downloaded.
 func (t *Topics) DeletedSince(ctx context.Context, ms int64) (map[string]cluster.TopicDeletion, error) {
-	t.mu.Lock()
-	deleted, _, err := t.trash.Read(ctx, t.Store)
-	t.mu.Unlock()
+	deleted, err := t.readTrash(ctx)
 	last := map[string]cluster.TopicDeletion{}
 	for _, d := range deleted {
 		isDeleted := d.RestoredAs != d.Topic && !d.Displaced && d.Merged == nil && d.Source == nil
@@ -169,9 +175,7 @@ func (t *Topics) DeletedSince(ctx context.Context, ms int64) (map[string]cluster
 // Replaced returns the time at which the last topic of the same name was deleted, for those of the sorted topics that
 // exist and had one. It only knows the topics in the trash. It leaves out topics in doubt; see storeDoubt.
 func (t *Topics) Replaced(ctx context.Context, topics []string) (map[string]int64, error) {
-	t.mu.Lock()
-	deleted, _, err := t.trash.Read(ctx, t.Store)
-	t.mu.Unlock()
+	deleted, err := t.readTrash(ctx)
 	if err != nil {
 		return nil, err
 	}

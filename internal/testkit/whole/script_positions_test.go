@@ -239,8 +239,17 @@ func TestATransactionalProducerCommitsAgainWhenItsConsumerHasFetchedTheOffset(t 
 	})
 }
 
-// The group has no offset that would tell the next coordinator of the deletion.
 func TestAMemberSkipsNothingIfItsCoordinatorDiesWithTheResetOfADeletion(t *testing.T) {
+	loseResetOfDeletion(t, func(*topic) {})
+}
+
+func TestAMemberSkipsNothingIfTheTopicIsPurgedBeforeTheNextCoordinatorLoads(t *testing.T) {
+	loseResetOfDeletion(t, (*topic).purge)
+}
+
+// loseResetOfDeletion kills a coordinator before it has replicated the reset of a deletion. The group has no offset
+// that would tell the next one. meanwhile runs after the deletion.
+func loseResetOfDeletion(t *testing.T, meanwhile func(*topic)) {
 	simulate(t, with("four-brokers"), func(w *world) {
 		orders := w.newTopic("orders")
 		old := orders.produce(20)
@@ -260,7 +269,7 @@ func TestAMemberSkipsNothingIfItsCoordinatorDiesWithTheResetOfADeletion(t *testi
 			return found.Err
 		})
 		repair := coordinator.cutLinks(coordinator.peers()...)
-		w.together(orders.delete, func() {
+		w.together(func() { orders.delete(); meanwhile(orders) }, func() {
 			w.sleep(5 * time.Second) // the deletion first waits for its leaders
 			coordinator.kill()
 			repair()

@@ -49,6 +49,7 @@ type Options struct {
 type Coordinator struct {
 	o        Options
 	shards   *shard.Manager[*groups]
+	deleted  seenDeletions
 	counters counters
 }
 
@@ -75,6 +76,7 @@ func (c *Coordinator) Run(ctx context.Context) error {
 
 // partitionsRemoved removes the committed offsets of the partitions. It does not block.
 func (c *Coordinator) partitionsRemoved(changes metadata.Changes) {
+	c.deleted.add(changes.RemovedIDs, time.Now().UnixMilli())
 	e := group.PartitionsDeleted{Partitions: changes.Removed, TopicIDs: changes.RemovedIDs, Successors: map[string]cluster.TopicID{}}
 	for name, deleted := range changes.RemovedIDs {
 		if id := c.o.Cache.Image().TopicID(name); !id.IsZero() && id != deleted {

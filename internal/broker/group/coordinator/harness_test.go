@@ -40,6 +40,8 @@ type testBroker struct {
 	gone      func(topics []string) ([]string, error)    // the metadata store's answer; nil: all topics exist
 	replaced  map[string]int64                           // the store's answer about topics that were created again
 	ids       func() (map[string]cluster.TopicID, error) // the store's answer about the ids of topics; nil: it has none
+	trashed   map[string]cluster.TopicDeletion           // the store's answer about recent deletions
+	trashErr  error                                      // or its failure
 	afterRead func()                                     // changes the store after a read of gone or ids
 	dropped   chan []group.DroppedOffset                 // the offsets of deleted topics, if the test makes the channel
 	saving    chan func()                                // reports that they are saved, if the test makes the channel; otherwise they are saved at once
@@ -346,8 +348,8 @@ func (s storedTopics) Fates(_ context.Context, topics map[string]cluster.TopicCo
 	return f, err
 }
 
-func (storedTopics) DeletedSince(context.Context, int64) (map[string]cluster.TopicDeletion, error) {
-	return nil, nil
+func (s storedTopics) DeletedSince(context.Context, int64) (map[string]cluster.TopicDeletion, error) {
+	return s.b.trashed, s.b.trashErr
 }
 
 func (s storedTopics) Replaced(context.Context, []string) (map[string]int64, error) {

@@ -152,13 +152,23 @@ func (s *groups) replacedUnseen(ctx context.Context, committed []group.Committed
 
 // deletedAfter returns the deletions that may have come after the last record of the log. A coordinator has seen the
 // earlier ones, and members that have joined since then must not lose their positions.
+//
+// This broker knows the deletions since its start, and the trash has the earlier ones. The load goes on without the
+// trash: otherwise one failing read would keep all groups of the partition from their coordinator.
 func (s *groups) deletedAfter(ctx context.Context, lastRecordMs int64) map[string]cluster.TopicDeletion {
 	ctx, cancel := context.WithTimeout(ctx, topicsGoneTimeout)
 	defer cancel()
-	deleted, err := s.c.o.Topics.DeletedSince(ctx, lastRecordMs-clockSkew.Milliseconds())
+	since := lastRecordMs - clockSkew.Milliseconds()
+	trashed, err := s.c.o.Topics.DeletedSince(ctx, since)
 	if err != nil {
-		s.Log().Warn("cannot read from the metadata store which topics were just deleted; consumers may keep their "+
-			"positions in the next topics with those names", "err", err)
+		s.Log().Warn("cannot read the trash from the metadata store; if a topic was deleted just before this broker "+
+			"started, consumers may keep their positions in the next topic with that name", "err", err)
+	}
+	deleted := s.c.deleted.since(since)
+	for name, d := range trashed {
+		if seen := deleted[name]; seen.ID == d.ID || seen.AtMs < d.AtMs {
+			deleted[name] = d
+		}
 	}
 	return deleted
 }
