@@ -14,6 +14,7 @@ import (
 	"klamm/internal/coord/etcdstore"
 
 	"go.etcd.io/etcd/api/v3/version"
+	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 )
 
@@ -39,7 +40,7 @@ func (l *links) close() { l.client.CloseIdleConnections() }
 // members requests the list of all members from a member.
 func (l *links) members(ctx context.Context, p Peer) (rules.List, error) {
 	var out []*membership.Member
-	if err := l.get(ctx, p, "/members", &out); err != nil {
+	if _, err := l.get(ctx, p, "/members", &out); err != nil {
 		return nil, err
 	}
 	return listOfServer(out), nil
@@ -50,32 +51,46 @@ func (l *links) members(ctx context.Context, p Peer) (rules.List, error) {
 func (l *links) versionDecided(ctx context.Context, peers []Peer) bool {
 	return slices.ContainsFunc(peers, func(p Peer) bool {
 		var v version.Versions
-		return l.get(ctx, p, "/version", &v) == nil && v.Cluster != "not_decided"
+		_, err := l.get(ctx, p, "/version", &v)
+		return err == nil && v.Cluster != "not_decided"
 	})
 }
 
-// get decodes a member's JSON response into out.
-func (l *links) get(ctx context.Context, p Peer, path string, out any) error {
+// outside returns the peers that answer as members of another etcd cluster.
+func (l *links) outside(ctx context.Context, peers []Peer, cluster types.ID) []string {
+	var out []string
+	for _, p := range peers {
+		header, err := l.get(ctx, p, "/members", new([]*membership.Member))
+		if err == nil && header.Get("X-Etcd-Cluster-ID") != cluster.String() {
+			out = append(out, p.String())
+		}
+	}
+	slices.Sort(out)
+	return out
+}
+
+// get decodes a member's JSON response into out, and returns its header.
+func (l *links) get(ctx context.Context, p Peer, path string, out any) (http.Header, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, l.tls.URL(p.Addr)+path, nil)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	resp, err := l.client.Do(req)
 	if err != nil {
-		return etcdstore.DialReason(err)
+		return nil, etcdstore.DialReason(err)
 	}
 	defer func() { _ = resp.Body.Close() }() // read to its end below, or not needed
 	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("answered %s: no etcd member listens there", resp.Status)
+		return nil, fmt.Errorf("answered %s: no etcd member listens there", resp.Status)
 	}
 	body, err := io.ReadAll(io.LimitReader(resp.Body, answerBytesMax))
 	if err != nil {
-		return etcdstore.DialReason(err)
+		return nil, etcdstore.DialReason(err)
 	}
 	if err := json.Unmarshal(body, out); err != nil {
-		return errors.New("did not answer as an etcd member")
+		return nil, errors.New("did not answer as an etcd member")
 	}
-	return nil
+	return resp.Header, nil
 }
 
 // ask sends the request to all peers at the same time. For each it sets either answers[i] or errs[i].

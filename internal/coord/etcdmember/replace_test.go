@@ -5,9 +5,11 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
+	"klamm/internal/base/wait"
 	"klamm/internal/coord"
 	"klamm/internal/testkit/testport"
 	"klamm/internal/testkit/testsize"
@@ -106,6 +108,42 @@ func TestTheAdviceOfAMemberOnANewMachineLetsItStart(t *testing.T) {
 	former := g.peers[2].Addr
 	g.peers[2].Addr = testport.Address(t)
 	g.wantStartError(2, nil, "that of broker 3 is at "+former, "etcd.member.replace=true")
+	g.replace = true
+	g.start(2)
+	g.awaitVoter(2)
+}
+
+func TestAMemberThatHasBegunItsOwnClusterNamesTheOtherOne(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t, 3)
+	g.start(0, 1, 2)
+	g.loseVolume(2)
+	g.stop(1)
+	g.stop(0)
+	g.peers[2].Addr = testport.Address(t)
+
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	reasons, ended := make(chan string, 100), make(chan error, 1)
+	go func() {
+		_, err := StartMember(wait.WithListener(ctx, func(reason string) { reasons <- reason }), g.config(2))
+		close(reasons)
+		ended <- err
+	}()
+	<-reasons // it has begun alone
+	g.start(0, 1)
+	want, last := "another etcd cluster answers at "+g.peers[0].String()+", "+g.peers[1].String(), ""
+	for last = range reasons {
+		if strings.Contains(last, want) {
+			break
+		}
+	}
+	cancel()
+	if err := <-ended; !strings.Contains(last, want) {
+		t.Fatalf("the start ended with %v, and last waited for this: %s", err, last)
+	}
+
+	g.loseVolume(2)
 	g.replace = true
 	g.start(2)
 	g.awaitVoter(2)
