@@ -212,7 +212,9 @@ func TestANewReplicaWithTwoLeadersServesNoDeletedKey(t *testing.T) {
 			}
 			w.broker(1).kill()
 		})
-		people.awaitISRsWithout(w.broker(1))
+		people.awaitPartitions("see broker 3 take the place of broker 1 in the ISRs", func(p partitionState) bool {
+			return slices.Contains(p.ISR, 3) && !slices.Contains(p.ISR, 1)
+		})
 		people.awaitWrites()
 		people.checkReplicas()
 	})
