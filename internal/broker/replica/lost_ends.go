@@ -89,8 +89,10 @@ func (m *Manager) checkLostEnd(p *Partition, req *AppendRequest, part *AppendPar
 		return nil
 	case !req.FromTrash:
 		return errAwaitsVerdict
-	case !cluster.MarkerCanEnd(h.ProducerEpoch, producer.ProducerEpoch):
-		return &commitlog.Error{Code: cluster.InvalidProducerEpoch, Message: "The saved marker is that of another transaction."}
+	case !part.RaisesEpoch || h.ProducerEpoch != producer.ProducerEpoch+1:
+		// Only with transaction.version 2 does an epoch identify a transaction. Before that, the marker may be that of a
+		// later one, whose records are lost together with this one's marker. The leader then asks the coordinators.
+		return &commitlog.Error{Code: cluster.InvalidProducerEpoch, Message: "The saved marker may end another transaction."}
 	}
 	return nil // the coordinator may have forgotten this outcome by now
 }

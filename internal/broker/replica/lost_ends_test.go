@@ -112,3 +112,33 @@ func TestOnlyItsOwnMarkerEndsAnOpenTransaction(t *testing.T) {
 		}
 	})
 }
+
+func TestAfterALossOnlyItsEpochTiesASavedMarkerToATransaction(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		epoch       int16
+		raisesEpoch bool
+		ends        bool
+	}{{0, false, false}, {1, false, false}, {1, true, true}, {2, true, false}} {
+		withBroker(t, brokerOptions{}, func(t *testing.T, b *testBroker) {
+			b.lead(leadState{topic: "t", leader: 1, isr: []int32{1}, isNew: true})
+			builder := record.NewBuilder(record.BuilderOptions{Idempotent: true, Transactional: true, ProducerID: 7})
+			builder.Append(time.Now().UnixMilli(), nil, nil)
+			batch, _ := builder.Build() // the append would fail
+			b.appendOne(&AppendRequest{Origin: record.Client}, &AppendPartition{TP: tpT, Records: batch, Guard: producer.Unverified})
+			b.lead(leadState{topic: "t", leader: 1, le: 1, isr: []int32{1}})
+			b.recovery.LatestLostEnd = (&fakeLostEnds{latest: &cluster.LostEnd{Epoch: 1, End: 1}}).Latest
+
+			commit := record.EndTxnMarker{ProducerID: 7, ProducerEpoch: c.epoch, Type: record.Commit}
+			result, _ := b.appendOne(&AppendRequest{Origin: record.Coordinator, FromTrash: true},
+				&AppendPartition{TP: tpT, Records: commit.Batch(), RaisesEpoch: c.raisesEpoch})
+			want := cluster.InvalidProducerEpoch
+			if c.ends {
+				want = cluster.None
+			}
+			if open := b.UnfinishedTransactions(); result.Err != want || (len(open) == 0) != c.ends {
+				t.Errorf("%+v: the marker gets %v, and leaves %v", c, result.Err, open)
+			}
+		})
+	}
+}
