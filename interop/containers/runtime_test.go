@@ -40,6 +40,10 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, becomeContainer())
 		os.Exit(1)
 	}
+	if err := testcluster.Releases[testcluster.LastRelease].DownloadModules(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
 	testcluster.MainIsolated(m, func() error {
 		return ip(1, "link add br0 address 02:00:00:00:00:01 type bridge", "addr add "+gateway+"/24 dev br0", "link set br0 up")
 	})

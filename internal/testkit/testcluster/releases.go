@@ -1,6 +1,7 @@
 package testcluster
 
 import (
+	"fmt"
 	"os/exec"
 	"path/filepath"
 	"testing"
@@ -30,4 +31,14 @@ func (r Release) Build(t testing.TB) Program {
 		t.Fatalf("build %s: %v\n%s", r.Commit, err, out)
 	}
 	return Program(filepath.Join(dir, "klamm"))
+}
+
+// DownloadModules fetches the modules of the release and of this source, for tests that build them without a network.
+func (r Release) DownloadModules() error {
+	const script = `go mod download; dir=$(mktemp -d); trap 'rm -r "$dir"' EXIT
+		git -C "$(git rev-parse --show-toplevel)" archive "$1" go.mod go.sum | tar -x -C "$dir"; go -C "$dir" mod download`
+	if out, err := exec.Command("bash", "-ec", script, "download", r.Commit).CombinedOutput(); err != nil {
+		return fmt.Errorf("download the modules of %s: %w\n%s", r.Commit, err, out)
+	}
+	return nil
 }
