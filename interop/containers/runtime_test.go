@@ -164,8 +164,8 @@ func startContainer(s spec) (*container, error) {
 	// An address keeps its link address, so that the neighbours of a restarted container find it at once.
 	pid, host := c.cmd.Process.Pid, net.ParseIP(s.Address).To4()[3]
 	link := fmt.Sprint("veth", host)
-	// The network of an ended container can live on until its last sockets have closed. On the bridge it would take packets
-	// of the next container with its address, and reset their connections.
+	// The network of an ended container can live on until its last sockets have closed. On the bridge it would take
+	// packets of the next container with its address, and reset their connections.
 	_ = ip(1, "link del "+link) // mostly it is gone
 	err = errors.Join(ip(1, fmt.Sprintf("link add %s type veth peer name eth0 netns %d", link, pid), "link set "+link+" master br0 up"),
 		ip(pid, "link set lo up", fmt.Sprintf("link set eth0 address 02:00:00:00:00:%02x up", host), "addr add "+s.Address+"/24 dev eth0"))
