@@ -235,11 +235,11 @@ func (e *Engine) awaitMajority(ctx context.Context) error {
 // explainNoQuorum logs what keeps a starting member from a quorum.
 func (e *Engine) explainNoQuorum(ctx context.Context) {
 	links, peers := e.group.links, e.peersNow()
-	if outside := links.outside(ctx, peers, e.server.Cluster().ID()); len(outside) > 0 {
+	if missing := links.missing(ctx, peers); len(missing) > 0 {
+		e.log.Warn("waiting for a quorum of the etcd members", "missing", wait.Explain(ctx, strings.Join(missing, "; ")))
+	} else if outside := links.outside(ctx, peers, e.server.Cluster().ID()); len(outside) > 0 {
 		e.log.Warn(wait.Explain(ctx, fmt.Sprintf("waiting for a quorum of the etcd members, but another etcd cluster "+
 			"answers at %s; see docs/reference/etcd.md#two-etcd-clusters", strings.Join(outside, ", "))))
-	} else if missing := links.missing(ctx, peers); len(missing) > 0 {
-		e.log.Warn("waiting for a quorum of the etcd members", "missing", wait.Explain(ctx, strings.Join(missing, "; ")))
 	} else {
 		e.log.Warn(wait.Explain(ctx, "waiting for the etcd members to elect a leader; all of them are reachable"))
 	}
