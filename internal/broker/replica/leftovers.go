@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/storage/commitlog"
 )
@@ -45,6 +47,38 @@ func (m *Manager) MovedAway() (logs []*commitlog.Log) {
 		}
 	}
 	return logs
+}
+
+// removeUnassignedLocked removes the logs of partitions that the request announces as deleted, and that it has on other
+// brokers only. It returns their partitions.
+//
+// A reassignment has moved such a replica away, and its StopReplica request was lost. The deletion sends no other one,
+// and MovedAway cannot find a partition that has left the metadata. So the records would outlive the purge. No restore
+// needs them, because it only uses the assigned replicas.
+func (m *Manager) removeUnassignedLocked(req *kmsg.UpdateMetadataRequest) (removed []cluster.TopicPartition) {
+	var stops []stop
+	for _, t := range req.TopicStates {
+		for _, p := range t.PartitionStates {
+			isDeleted := cluster.BrokerID(p.Leader) == cluster.LeaderDuringDelete
+			if !isDeleted || len(p.Replicas) == 0 || slices.Contains(p.Replicas, int32(m.cfg.ID)) {
+				continue
+			}
+			tp, id := cluster.TopicPartition{Topic: t.Topic, Partition: p.Partition}, cluster.TopicID(t.TopicID)
+			if log, has := m.logs.Get(tp); has && !log.Kept() && !id.IsZero() && log.TopicID() == id {
+				stops = append(stops, stop{tp: tp, epoch: cluster.NoLeaderEpoch, delete: true})
+			}
+		}
+	}
+	if len(stops) == 0 {
+		return nil
+	}
+	for i, accepted := range m.stopLocked(stops, make([]cluster.ErrorCode, len(stops))) {
+		if accepted {
+			removed = append(removed, stops[i].tp)
+		}
+	}
+	m.log.Info("deleting replicas of a deleted topic that were reassigned to other brokers", "replicas", len(removed))
+	return removed
 }
 
 // TopicID returns the topic id of the partition's log on this broker. It is zero if there is no log, or if the log has

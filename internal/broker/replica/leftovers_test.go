@@ -98,6 +98,38 @@ func TestOnlyLaterMetadataOfTheSameTopicMovesAReplicaAway(t *testing.T) {
 	}
 }
 
+func TestTheDeletionOfATopicRemovesOnlyItsUnassignedReplicasAtOnce(t *testing.T) {
+	id, deleted := cluster.TopicID{1}, int32(cluster.LeaderDuringDelete)
+	for name, test := range map[string]struct {
+		id       cluster.TopicID
+		leader   int32
+		replicas []int32
+		stays    bool
+	}{
+		"on other brokers":          {id, deleted, []int32{2, 3}, false},
+		"assigned to this broker":   {id, deleted, []int32{2, 1}, true},
+		"without an assignment":     {id, deleted, nil, true},
+		"another topic of the name": {cluster.TopicID{2}, deleted, []int32{2, 3}, true},
+		"without a topic id":        {cluster.TopicID{}, deleted, []int32{2, 3}, true},
+		"not deleted":               {id, 2, []int32{2, 3}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newTestBroker(t, brokerOptions{})
+			b.alive(1)
+			b.lead(leadState{topic: "t", id: id, leader: 1, isr: []int32{1}, le: 5, isNew: true})
+			req := kmsg.NewPtrUpdateMetadataRequest()
+			req.Version, req.ControllerEpoch, req.BrokerEpoch = 8, 1, -1
+			req.TopicStates = []kmsg.UpdateMetadataRequestTopicState{{Topic: "t", TopicID: test.id,
+				PartitionStates: []kmsg.UpdateMetadataRequestTopicPartition{
+					{Leader: test.leader, Replicas: test.replicas}}}}
+			b.HandleUpdateMetadata(req)
+			if _, stays := b.logs.Get(cluster.TopicPartition{Topic: "t"}); stays != test.stays {
+				t.Errorf("the log stays: %v, want %v", stays, test.stays)
+			}
+		})
+	}
+}
+
 func TestLeftoversThatMayLieInAFailedDirAreAskedForAgain(t *testing.T) {
 	b := newTestBroker(t, brokerOptions{offlineDir: true})
 	if n, err := b.RemoveLeftovers("gone", cluster.TopicID{1}, []int32{0}, nil); n != 0 || !errors.Is(err, ErrMayLieOffline) {

@@ -32,10 +32,11 @@ func (m *Manager) HandleUpdateMetadata(req *kmsg.UpdateMetadataRequest, on Contr
 	m.unannounced.remove(changes.Partitions)
 	m.unannounced.remove(changes.Removed)
 	m.AnnounceRemovals(changes)
+	removed := m.removeUnassignedLocked(req)
 	adopted := m.adoptOrphansLocked()
 	m.noteCaughtUp(changes.Partitions)
 	m.control.Unlock()
-	for _, tp := range adopted.wake {
+	for _, tp := range append(removed, adopted.wake...) {
 		m.wakeAll(tp)
 	}
 	if changed := changedRegistrations(before, m.metadata.Image()); len(changed) > 0 {

@@ -3,6 +3,7 @@ package whole
 import (
 	"context"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -81,4 +82,25 @@ func TestAReplicaThatWasMovedOutOfAFailedDirGivesWayToALaterTopic(t *testing.T) 
 			})
 		})
 	}
+}
+
+// The next controller does not know of the lost StopReplica requests, and the deletion sends none to a broker that is
+// no longer assigned.
+func TestAPurgeRemovesAReplicaWhoseStopReplicaWasLost(t *testing.T) {
+	simulate(t, plan{}, func(w *world) {
+		orders, controller := w.newTopic("orders"), w.controller()
+		others := slices.DeleteFunc(w.brokers(), func(m *machine) bool { return m == controller })
+		former, staying := others[0], others[1]
+		orders.produce(100)
+		repair := controller.cutLinks(former.host())
+		orders.moveTo(staying.id, controller.id)
+		controller.kill()
+		repair()
+		controller.start()
+		w.awaitRecovery()
+		orders.delete()
+		orders.purge()
+		w.awaitEmptyDisks()
+		w.awaitSilentDoctor()
+	})
 }
