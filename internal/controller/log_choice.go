@@ -259,7 +259,7 @@ func choose(r replicaView, unclean bool) logChoice {
 }
 
 // mostComplete returns the replica with the longest log. Among equal ones it prefers a member of the ISR that still has
-// records, which an undo may need, then any member, then a complete one, and then the first.
+// records, which an undo may need, then any member, then one that should lack nothing, and then the first.
 func mostComplete(rs []replicaView) replicaView {
 	best := rs[0]
 	for _, r := range rs[1:] {
@@ -272,8 +272,8 @@ func mostComplete(rs []replicaView) replicaView {
 			best = r
 		case r.InSync && !best.InSync:
 			best = r
-		case r.InSync && r.Log.Epoch == best.Log.Epoch && r.missing() == cluster.NothingMissing &&
-			best.missing() != cluster.NothingMissing:
+		case r.InSync && r.Log.Epoch == best.Log.Epoch && r.missing() <= cluster.EndUnproven &&
+			r.missing() < best.missing():
 			best = r
 		}
 	}

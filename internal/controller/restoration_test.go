@@ -43,6 +43,7 @@ func TestTheLogsInTheTrashElectTheLeaderOfARestoredPartition(t *testing.T) {
 		"absent members have reported none":          {held: [3]held{down(none), down(none), none}, want: "[1 2 3] 3 [3] 1007 recovering"},
 		"all are away":                               {held: [3]held{down(none), down(none), down(none)}, want: "silent [] away [2 1]"},
 		"a power cut has shortened the members":      {held: [3]held{log(4, cluster.EndMissing), log(3, cluster.EndMissing), has(5)}, want: "[1 2 3] 3 [3] 1007 incomplete"},
+		"one has the end that it had reported":       {held: [3]held{log(9, cluster.EndUnproven), log(9, cluster.EndMissing), has(5)}, want: "[1 2 3] 1 [1] 1007"},
 		"the store was put back":                     {held: [3]held{has(9), lost, later}, restored: true, want: "[1 2 3] 3 [3] 1009"},
 		"equal logs stay in the ISR":                 {held: [3]held{has(9), has(9), has(9)}, restored: true, want: "[1 2 3] 2 [2 1] 1007"},
 		"so do empty ones":                           {held: [3]held{none, none, none}, restored: true, want: "[1 2 3] 2 [2 1] 1007"},

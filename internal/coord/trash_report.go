@@ -87,7 +87,7 @@ func DecodeTrashReport(data []byte) (TrashReport, error) {
 }
 
 // After returns the report with the losses that the broker's earlier report shows, because the broker itself forgets
-// them. Records in a log dir that is offline may return, so they are not lost.
+// them, and without the doubts that it removes. Records in a log dir that is offline may return, so they are not lost.
 func (r TrashReport) After(before TrashReport) TrashReport {
 	if before.Marker != r.Marker {
 		return r
@@ -114,7 +114,21 @@ func (r TrashReport) After(before TrashReport) TrashReport {
 		}
 		r.Logs[n] = now
 	}
+	for n, now := range r.Logs {
+		if now.Missing == cluster.EndMissing && before.provesEnd(n, now) {
+			now.Missing = cluster.EndUnproven
+			r.Logs[n] = now
+		}
+	}
 	return r
+}
+
+// provesEnd reports whether a log that is in doubt after a power cut still ends where it did when it was complete.
+// Nothing is appended in the trash, and a power cut or an older copy leaves the beginning of a log, so it then has all
+// its records. Its broker cannot know that, and only leads if it is chosen. So the log is not reported as complete.
+func (r TrashReport) provesEnd(n int32, now cluster.ReplicaLog) bool {
+	was := r.Replica(n, cluster.NoBrokerEpoch).Log
+	return was != nil && was.Missing <= cluster.EndUnproven && was.Epoch == now.Epoch && was.End == now.End
 }
 
 // Replica returns the report about one partition. registration is the broker's present epoch, or NoBrokerEpoch if it

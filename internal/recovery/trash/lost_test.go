@@ -6,6 +6,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
 )
 
 func TestRecordsAreLostOnlyIfTheirLogDirIsOnline(t *testing.T) {
@@ -35,6 +36,42 @@ func TestRecordsAreLostOnlyIfTheirLogDirIsOnline(t *testing.T) {
 		}
 		if d := cmp.Diff(tc.want, got); d != "" {
 			t.Errorf("%s: %s", name, d)
+		}
+	}
+}
+
+func TestAnEarlierReportProvesThatAPowerCutHasTakenNothing(t *testing.T) {
+	report := func(epoch cluster.LeaderEpoch, end int64, missing cluster.MissingRecords) coord.TrashReport {
+		r := coord.TrashReport{Whole: true, Partitions: map[int32]int64{},
+			Logs: map[int32]cluster.ReplicaLog{0: {Epoch: epoch, End: end, Missing: missing}}}
+		if end > 0 {
+			r.Partitions[0] = end
+		}
+		return r
+	}
+	const proven, doubted = cluster.EndUnproven, cluster.EndMissing
+	complete, cut := report(3, 9, cluster.NothingMissing), report(3, 9, doubted)
+	empty := report(cluster.NoLeaderEpoch, 0, doubted)
+	otherDeletion := complete
+	otherDeletion.Marker++
+	for name, tc := range map[string]struct {
+		before, now coord.TrashReport
+		want        cluster.MissingRecords
+	}{
+		"the same end":           {complete, cut, proven},
+		"a second power cut":     {cut.After(complete), cut, proven},
+		"it was always empty":    {coord.TrashReport{Whole: true}, empty, proven},
+		"a shorter log":          {complete, report(3, 8, doubted), doubted},
+		"an empty log":           {complete, empty, doubted},
+		"another leader epoch":   {complete, report(2, 9, doubted), doubted},
+		"it was in doubt before": {cut, cut, doubted},
+		"a log dir was offline":  {coord.TrashReport{}, empty, doubted},
+		"it was lost before":     {coord.TrashReport{Whole: true, Lost: []int32{0}}, empty, doubted},
+		"another deletion":       {otherDeletion, cut, doubted},
+		"a segment is lost":      {complete, report(3, 9, cluster.SegmentsMissing), cluster.SegmentsMissing},
+	} {
+		if got := tc.now.After(tc.before).Logs[0].Missing; got != tc.want {
+			t.Errorf("%s: %s, want %s", name, got, tc.want)
 		}
 	}
 }
