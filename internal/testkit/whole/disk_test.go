@@ -1,8 +1,6 @@
 package whole
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -14,8 +12,6 @@ import (
 	"time"
 
 	"klamm/internal/base/vfs"
-	"klamm/internal/klammapi"
-	"klamm/internal/storage/logfile"
 )
 
 // logDirs are those of each broker. Each is on a disk of its own.
@@ -93,21 +89,6 @@ func (m *machine) syncDisks() {
 		if d.is(diskWorks) {
 			d.files.SyncUnseen()
 			d.unfreed.Store(0)
-		}
-	}
-}
-
-// mayLoseWrites tells the model that disks are about to lose power or to be replaced.
-func (w *world) mayLoseWrites(all disks) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, d := range all {
-		text, _ := vfs.ReadFile(d.files, logfile.Audit) // at most one has it
-		for line := range bytes.Lines(text) {
-			var c klammapi.Change
-			if json.Unmarshal(line, &c) == nil {
-				w.formerAudit = append(w.formerAudit, c)
-			}
 		}
 	}
 }
