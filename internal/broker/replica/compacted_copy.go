@@ -117,15 +117,16 @@ func truncateFollower(log *commitlog.Log, offset int64) (cut bool, _ error) {
 	return log.TruncateTo(offset)
 }
 
-// copyAgain empties a follower's log. It may lack records until it has reached the end of the leader's.
-func (f *fetcher) copyAgain(part *followed, why error) {
+// copyAgain empties a follower's log. It may lack records until it has reached the end of the leader's. diverges is the
+// offset from which the leader lacks the log's records, or math.MaxInt64.
+func (f *fetcher) copyAgain(part *followed, why error, diverges int64) {
 	p := part.p
 	err := p.asFollower(part, func(log *commitlog.Log) error {
 		f.m.log.Warn("copying a compacted log again, so that this replica has the same keys as its leader",
 			"topic", part.tp.Topic, "partition", part.tp.Partition, "reason", why, "bytes", log.Size())
 		isUnfinishedCopy := p.origin.state == copying || contains(p.mu.assignment.Adding, p.env.self)
 		p.origin = origin{}
-		return log.TruncateForNewCopy(why.Error(), !isUnfinishedCopy)
+		return log.TruncateDivergedForNewCopy(why.Error(), !isUnfinishedCopy, diverges)
 	})
 	if errors.Is(err, errNotFollowing) {
 		return

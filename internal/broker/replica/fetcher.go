@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -472,7 +473,7 @@ func (f *fetcher) take(ctx context.Context, part *followed, asked *FetchPartitio
 	case errors.Is(err, errNotFollowing):
 		return // a request of the controller is removing the partition from this fetcher
 	case errors.Is(err, errMissedCompaction):
-		f.copyAgain(part, err)
+		f.copyAgain(part, err, math.MaxInt64)
 		return
 	case errors.Is(err, errMovedOn):
 		f.catchUp(part)

@@ -56,7 +56,7 @@ func (f *fetcher) truncate(part *followed, leader EpochEndOffset) {
 		return nil
 	})
 	if errors.Is(err, errLostSuccessors) {
-		f.copyAgain(part, err)
+		f.copyAgain(part, err, offset)
 		return
 	}
 	if errors.Is(err, errNotFollowing) {
@@ -219,7 +219,7 @@ func (f *fetcher) restart(ctx context.Context, part *followed) {
 		return err
 	})
 	if errors.Is(err, errLostSuccessors) {
-		f.copyAgain(part, err)
+		f.copyAgain(part, err, end)
 		return
 	}
 	if errors.Is(err, errNotFollowing) {

@@ -73,3 +73,27 @@ func (v *view) unreported(cuts []cluster.LostEnd) []cluster.LostEnd {
 		})
 	})
 }
+
+// withCutsJoined returns the losses as users see them, in the same order. A leader that was elected uncleanly reports a
+// loss from its log end offset on. But its last records may be ones that the ISR had replaced, and only the cuts of its
+// followers show that. A cut that reaches the leader's offset is a part of that loss, and not due to acks=1.
+func withCutsJoined(losses []*loss) (joined []*loss) {
+	unclean := map[partitionKey]end{} // the latest of each partition so far
+	for _, stored := range losses {
+		l := new(*stored)
+		l.ends = make([]cluster.LostEnd, 0, len(stored.ends)) // so that the pointers below stay valid
+		for _, e := range stored.ends {
+			key := keyOf(e.TopicPartition, e.TopicID)
+			if to, ok := unclean[key]; ok && e.Cause == cluster.LeaderChange && to.loss.Dismissed == l.Dismissed &&
+				to.Epoch >= e.Epoch && e.FormerEnd >= to.End {
+				to.End, to.FormerEnd = min(to.End, e.End), max(to.FormerEnd, e.FormerEnd)
+				continue
+			}
+			if l.ends = append(l.ends, e); e.Cause == cluster.UncleanElection {
+				unclean[key] = end{&l.ends[len(l.ends)-1], l}
+			}
+		}
+		joined = append(joined, l)
+	}
+	return joined
+}

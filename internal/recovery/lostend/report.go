@@ -19,7 +19,7 @@ func (r *Register) isReported(l *loss) bool { return !l.Dismissed && r.age(l) < 
 // pass the filters. A partition whose log is whole is listed if it has lost a transaction with its coordinator.
 func (r *Register) List(sees, seesGroup func(string) bool) []klammapi.Loss {
 	all := []klammapi.Loss{}
-	for _, l := range r.view.Load().losses {
+	for _, l := range withCutsJoined(r.view.Load().losses) {
 		for _, row := range l.rows(seesGroup) {
 			if sees(row.Topic) {
 				row.At, row.Dismissed = time.UnixMilli(l.AtMs).UTC(), !r.isReported(l)

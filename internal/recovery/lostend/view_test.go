@@ -132,6 +132,35 @@ func TestTruncatedRecordsAreReportedOnce(t *testing.T) {
 	}
 }
 
+func TestOnlyACutThatReachesTheLossOfAnUncleanElectionJoinsIt(t *testing.T) {
+	for name, c := range map[string]struct {
+		epoch          cluster.LeaderEpoch
+		end, formerEnd int64
+		want           string
+	}{
+		"it overlaps":          {5, 90, 120, "[90-120]"},
+		"it ends there":        {5, 90, 100, "[90-100]"},
+		"it ends earlier":      {5, 20, 30, "[100-0 20-30]"},
+		"it has later records": {7, 110, 120, "[100-0 110-120]"},
+	} {
+		election, cut := endOfOrders(6, 100), endOfOrders(c.epoch, c.end)
+		election.Cause, cut.Cause, cut.FormerEnd = cluster.UncleanElection, cluster.LeaderChange, c.formerEnd
+		stored := []*loss{lossAt(1000, election), lossAt(2000, cut)}
+		var got []string
+		for _, l := range withCutsJoined(stored) {
+			for _, e := range l.ends {
+				got = append(got, fmt.Sprint(e.End, "-", e.FormerEnd))
+			}
+		}
+		if fmt.Sprint(got) != c.want {
+			t.Errorf("%s: %v, want %s", name, got, c.want)
+		}
+		if stored[0].ends[0] != election {
+			t.Errorf("%s: the loss that the coordinators use has become %+v", name, stored[0].ends[0])
+		}
+	}
+}
+
 func TestASweepLeavesOrdinaryTransactionsAlone(t *testing.T) {
 	at := func(offset int64, beforeLoss bool) (t replica.UnfinishedTransaction) {
 		t.TP, t.FirstOffset, t.BeforeLoss = orders, offset, beforeLoss

@@ -71,17 +71,11 @@ func (l *Log) keepAcknowledged(offset int64) error {
 	if err != nil {
 		return err
 	}
-	acknowledged := l.HighWatermark()
-	if !l.leaderAcks.isBound {
-		acknowledged = max(acknowledged, l.leaderAcks.end)
-	}
-	switch {
+	switch acknowledged := l.acknowledgedFrom(offset); {
 	case l.IsFilled(): // the backup may have them, and the election after a fill reports what is lost
 		c.why = replacedByBackup
-	case acknowledged > offset:
-		epoch, _ := l.epochs.forOffset(acknowledged - 1)
-		c.why = "the new leader lacks these acknowledged records"
-		c.acknowledged = logfile.Acknowledged{End: acknowledged, Epoch: epoch}
+	case acknowledged.End > 0:
+		c.why, c.acknowledged = "the new leader lacks these acknowledged records", acknowledged
 	case hasPlainBatch && !cluster.IsInternalTopic(l.tp.Topic): // coordinators wait for all replicas
 		c.why = "the new leader lacks these records, which may have been acknowledged with acks=1"
 	default:
@@ -111,12 +105,27 @@ func (l *Log) keepAcknowledged(offset int64) error {
 	return a.take(c)
 }
 
+// acknowledgedFrom describes the records from an offset on that are known to have been acknowledged. It is zero if
+// there are none. The caller holds mu.
+func (l *Log) acknowledgedFrom(offset int64) logfile.Acknowledged {
+	end := l.HighWatermark()
+	if !l.leaderAcks.isBound {
+		end = max(end, l.leaderAcks.end)
+	}
+	if end <= offset {
+		return logfile.Acknowledged{}
+	}
+	epoch, _ := l.epochs.forOffset(end - 1)
+	return logfile.Acknowledged{End: end, Epoch: epoch}
+}
+
 // AcknowledgedCuts describes the sets of records that are known to have been acknowledged, the oldest first.
 func (m *Manager) AcknowledgedCuts() (cuts []cluster.LostEnd) {
 	for _, a := range m.SetAside() {
 		if a.acknowledged.End > 0 {
 			cuts = append(cuts, cluster.LostEnd{TopicPartition: a.log.tp, TopicID: a.log.TopicID(),
-				Cause: cluster.LeaderChange, Epoch: a.acknowledged.Epoch + 1, End: a.Offset, FormerEnd: a.acknowledged.End})
+				Cause: cluster.LeaderChange, Epoch: a.acknowledged.Epoch + 1,
+				End: max(a.Offset, a.acknowledged.From), FormerEnd: a.acknowledged.End})
 		}
 	}
 	return cuts

@@ -266,10 +266,11 @@ func (m *Manager) SetAside() []*SetAside {
 }
 
 // hasExpired reports whether the time of a set is over. Acknowledged records may have no other copy, and their producer
-// counts on the retention of their topic.
+// counts on the retention of their topic. But a whole compacted log has values that were deleted since, and might
+// never expire by its retention.
 func (s *SetAside) hasExpired(now time.Time) bool {
 	age := now.Sub(s.Since)
-	if s.acknowledged.End == 0 || s.Bytes == 0 {
+	if s.acknowledged.End == 0 || s.acknowledged.From > 0 || s.Bytes == 0 {
 		return age > AsideAge
 	}
 	r := s.log.Config().Retention()

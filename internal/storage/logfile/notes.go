@@ -40,6 +40,8 @@ func AboutCut(why string, offset int64, records int, size int64) string {
 type Acknowledged struct {
 	End   int64
 	Epoch cluster.LeaderEpoch // of the last one
+	// From is set if a whole log was cut off for a new copy. The leader only lacks its records from this offset on.
+	From int64
 }
 
 // About returns the lines that follow those of AboutCut.
@@ -47,7 +49,11 @@ func (a Acknowledged) About() string {
 	if a.End == 0 {
 		return ""
 	}
-	return fmt.Sprintf("acknowledged below: %d\nleader epoch: %d\n", a.End, a.Epoch)
+	text := fmt.Sprintf("acknowledged below: %d\nleader epoch: %d\n", a.End, a.Epoch)
+	if a.From > 0 {
+		text += fmt.Sprintf("diverges at: %d\n", a.From)
+	}
+	return text
 }
 
 // AboutLost returns the text of About for lost segments between two offsets.
@@ -63,7 +69,7 @@ func AboutAborted(producerID, firstOffset int64) string {
 // ParseAbout returns the numbers in About. Missing or damaged ones are 0.
 func ParseAbout(data []byte) (offset int64, records int, size int64, a Acknowledged) {
 	targets := map[string]any{"offset": &offset, "records": &records, "bytes": &size,
-		"acknowledged below": &a.End, "leader epoch": &a.Epoch}
+		"acknowledged below": &a.End, "leader epoch": &a.Epoch, "diverges at": &a.From}
 	for line := range strings.Lines(string(data)) {
 		if key, value, _ := strings.Cut(strings.TrimSpace(line), ": "); targets[key] != nil {
 			_, _ = fmt.Sscan(value, targets[key]) // only for display
