@@ -68,6 +68,20 @@ func TestAMovedReplicaGoesUnlessItWasGivenBack(t *testing.T) {
 	}
 }
 
+// leaderAfterMetadata returns a broker that has led t-0 in leader epoch 5, and then got its state by UpdateMetadata.
+func leaderAfterMetadata(t *testing.T, led, announced cluster.TopicID,
+	state kmsg.UpdateMetadataRequestTopicPartition) *testBroker {
+	b := newTestBroker(t, brokerOptions{})
+	b.alive(1)
+	b.lead(leadState{topic: "t", id: led, leader: 1, isr: []int32{1}, le: 5, isNew: true})
+	req := kmsg.NewPtrUpdateMetadataRequest()
+	req.Version, req.ControllerEpoch, req.BrokerEpoch = 8, 1, -1
+	req.TopicStates = []kmsg.UpdateMetadataRequestTopicState{{Topic: "t", TopicID: announced,
+		PartitionStates: []kmsg.UpdateMetadataRequestTopicPartition{state}}}
+	b.HandleUpdateMetadata(req)
+	return b
+}
+
 func TestOnlyLaterMetadataOfTheSameTopicMovesAReplicaAway(t *testing.T) {
 	id := cluster.TopicID{1}
 	for name, test := range map[string]struct {
@@ -82,15 +96,8 @@ func TestOnlyLaterMetadataOfTheSameTopicMovesAReplicaAway(t *testing.T) {
 		"another topic of the name":      {cluster.TopicID{2}, 6, []int32{2, 3}, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := newTestBroker(t, brokerOptions{})
-			b.alive(1)
-			b.lead(leadState{topic: "t", id: id, leader: 1, isr: []int32{1}, le: 5, isNew: true})
-			req := kmsg.NewPtrUpdateMetadataRequest()
-			req.Version, req.ControllerEpoch, req.BrokerEpoch = 8, 1, -1
-			req.TopicStates = []kmsg.UpdateMetadataRequestTopicState{{Topic: "t", TopicID: test.id,
-				PartitionStates: []kmsg.UpdateMetadataRequestTopicPartition{
-					{Leader: 2, LeaderEpoch: test.epoch, Replicas: test.replicas}}}}
-			b.HandleUpdateMetadata(req)
+			b := leaderAfterMetadata(t, id, test.id,
+				kmsg.UpdateMetadataRequestTopicPartition{Leader: 2, LeaderEpoch: test.epoch, Replicas: test.replicas})
 			if got := len(b.MovedAway()); got != test.want {
 				t.Errorf("%d replicas are moved away, want %d", got, test.want)
 			}
@@ -114,15 +121,8 @@ func TestTheDeletionOfATopicRemovesOnlyItsUnassignedReplicasAtOnce(t *testing.T)
 		"not deleted":               {id, 2, []int32{2, 3}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := newTestBroker(t, brokerOptions{})
-			b.alive(1)
-			b.lead(leadState{topic: "t", id: id, leader: 1, isr: []int32{1}, le: 5, isNew: true})
-			req := kmsg.NewPtrUpdateMetadataRequest()
-			req.Version, req.ControllerEpoch, req.BrokerEpoch = 8, 1, -1
-			req.TopicStates = []kmsg.UpdateMetadataRequestTopicState{{Topic: "t", TopicID: test.id,
-				PartitionStates: []kmsg.UpdateMetadataRequestTopicPartition{
-					{Leader: test.leader, Replicas: test.replicas}}}}
-			b.HandleUpdateMetadata(req)
+			b := leaderAfterMetadata(t, id, test.id,
+				kmsg.UpdateMetadataRequestTopicPartition{Leader: test.leader, Replicas: test.replicas})
 			if _, stays := b.logs.Get(cluster.TopicPartition{Topic: "t"}); stays != test.stays {
 				t.Errorf("the log stays: %v, want %v", stays, test.stays)
 			}
